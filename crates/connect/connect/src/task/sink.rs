@@ -220,13 +220,7 @@ impl<'a> SinkRun<'a> {
                 commit_due = commit_due.min(env.now() + COPY_COMMIT_DELAY);
             }
             self.positions.note(&records);
-            // A resync looks at the key of each record.
-            let takes_rows = task.takes_rows() && self.resync.is_none();
-            let mut batch = self.convert(records, takes_rows).await?;
-            super::distortions::screen(task, &*self.errors, &mut batch.records)?;
-            if let Some(resync) = &mut self.resync {
-                resync.filter(&mut batch.records);
-            }
+            let mut batch = self.batch_for(task, records).await?;
             let interruption = batch.interruption.take();
             let has_read = !batch.ends.is_empty();
             if has_read || self.opened.is_empty() {
@@ -251,6 +245,22 @@ impl<'a> SinkRun<'a> {
                 Box::pin(self.attempt_parked()).await;
             }
         }
+    }
+
+    /// Converts records, and leaves out those that the sink must not get.
+    async fn batch_for(
+        &mut self,
+        task: &mut dyn SinkTask,
+        records: Vec<ConsumedRecord>,
+    ) -> Result<Batch, Error> {
+        // A resync looks at the key of each record.
+        let takes_rows = task.takes_rows() && self.resync.is_none();
+        let mut batch = self.convert(records, takes_rows).await?;
+        super::distortions::screen(task, &*self.errors, &mut batch.records)?;
+        if let Some(resync) = &mut self.resync {
+            resync.filter(&mut batch.records);
+        }
+        Ok(batch)
     }
 
     /// Moves the offsets to commit past the transaction markers and aborted records that end a

@@ -38,6 +38,7 @@ mod schemaless;
 mod settings;
 mod source;
 mod sqlite;
+mod statement;
 mod steps;
 mod surplus;
 mod table;

@@ -8,16 +8,14 @@ use std::time::Duration;
 use async_trait::async_trait;
 use connector::fidelity::TYPE;
 use connector::{
-    Distortion, Error, Errors, OffsetUse, Placeholders, Refused, SinkRecord, SinkTask,
-    TopicPartition, Value,
+    Error, Errors, OffsetUse, Placeholders, Refused, SinkRecord, SinkTask, TopicPartition,
 };
 use connector_io::{Error as RemoteError, Retries};
 use env::Env;
 
 use crate::bulk;
 use crate::catalog::{Catalog, find};
-use crate::cell::{Cell, replaces_infinity};
-use crate::change::{Action, Change, Reader, Shape};
+use crate::change::{Action, Change, Reader};
 use crate::database::{Operation, Rows, Session, connect};
 use crate::dialect::Dialect;
 use crate::foreign_keys::{self, Role};
@@ -26,12 +24,10 @@ use crate::placeholder::{IncompleteRows, explained};
 use crate::postgres::sql_state;
 use crate::schemaless::is_untyped;
 use crate::settings::{Config, InsertMode, KeyMode};
+use crate::statement::{cells, statement_rows, written_columns};
 use crate::steps::{Step, steps};
 use crate::table::{ExistingColumn, TableName};
 use crate::{deferred, locks, triggers};
-
-/// The values of one statement take about as many bytes at most, unless one row has more.
-const STATEMENT_BYTES_MAX: usize = 3 << 20;
 
 pub(crate) struct Task {
     env: Env,
@@ -408,24 +404,6 @@ impl Task {
     }
 }
 
-/// Returns the positions of a statement's columns, and [`Rows::kept`].
-fn written_columns(
-    verb: Operation,
-    columns: &[&ExistingColumn],
-    keys: usize,
-    unchanged: &[usize],
-) -> (Vec<usize>, usize) {
-    let written = (0..columns.len()).filter(|at| *at < keys || !columns[*at].is_generated);
-    let (kept, mut order) = written.partition::<Vec<usize>, _>(|at| {
-        *at >= keys && (columns[*at].is_identity || unchanged.contains(at))
-    });
-    if verb == Operation::Update {
-        return (order, 0);
-    }
-    order.extend(&kept);
-    (order, kept.len())
-}
-
 fn truncation(dialect: Dialect, table: &TableName) -> String {
     let verb = match dialect {
         Dialect::Postgres => "TRUNCATE TABLE",
@@ -452,57 +430,6 @@ async fn read_triggers<'a>(
         }
     }
     triggers::ordinary(session, &tables).await
-}
-
-/// Converts a row. A value that its column would change rejects it, unless the config accepts that.
-fn cells(
-    config: &Config,
-    errors: &dyn Errors,
-    shape: &Shape,
-    order: &[usize],
-    columns: &[&ExistingColumn],
-    row: &[Value],
-) -> Result<Vec<Cell>, RemoteError> {
-    let cells = order.iter().zip(columns).map(|(at, column)| {
-        let (value, field) = (&row[*at], &shape.columns[*at]);
-        let cell = Cell::of(value, &field.schema, &column.class, config)
-            .map(|cell| column.precision.fit(cell))
-            .map_err(|reason| {
-                RemoteError::Rejected(format!("field {} has {reason}", field.name))
-            })?;
-        let (distortion, change) = if column.precision.loses_digits(value, &field.schema, &cell) {
-            (
-                Distortion::Rounding,
-                "round the value; use a wider type, or round it with a transform",
-            )
-        } else if replaces_infinity(&cell, value, &field.schema) {
-            (Distortion::DateRange, "store the nearest date in place of infinity")
-        } else {
-            return Ok(cell);
-        };
-        let name = &column.name;
-        let type_name = column.full_type_name.as_ref().unwrap_or(&column.type_name);
-        let cause = format!("column {name} {type_name} of table {} would {change}", shape.table);
-        match errors.distort(distortion, &format!("{}:{name}", shape.table), &cause) {
-            Ok(()) => Ok(cell),
-            Err(stop) => Err(RemoteError::Rejected(stop.to_string())),
-        }
-    });
-    let mut all = Vec::with_capacity(order.len());
-    for cell in cells {
-        all.push(cell?);
-    }
-    Ok(all)
-}
-
-/// How many rows fit into the next statement.
-fn statement_rows(config: &Config, rows: &[Vec<Cell>]) -> usize {
-    let mut bytes = 0;
-    let fits = |row: &&Vec<Cell>| {
-        bytes += row.iter().map(Cell::size).sum::<usize>();
-        bytes <= STATEMENT_BYTES_MAX
-    };
-    rows.iter().take(config.batch).take_while(fits).count().max(1)
 }
 
 /// Why a batch is not written.
