@@ -155,9 +155,8 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
             with_login(env, users, of_process, served, &routed)
         }
     };
-    running
-        .listen_at(env, budget::Service::Connect, (LISTENERS, listeners), (&[], &[]), &handler)
-        .await?;
+    let configured = (LISTENERS, listeners);
+    running.listen_at(env, budget::Service::Connect, configured, (&[], &[]), &handler).await?;
     let port = running.addresses.first().map(SocketAddr::port).unwrap_or_default();
     let advertised = advertised(&values, listeners, port);
     let id = worker_id(host, &advertised);

@@ -280,15 +280,8 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     host.view.add_metrics(console.assistant_metrics());
     console.use_amqp(host.needed(&system_topics::AMQP).api.clone());
     let (handler, hosts) = with_sign_on(&own, config, handler).map_err(start_error)?;
-    running
-        .listen_at(
-            &own,
-            budget::Service::Console,
-            (BESIDE_BROKER, listeners),
-            (&hosts, &[]),
-            &handler,
-        )
-        .await?;
+    let listeners = (BESIDE_BROKER, listeners);
+    running.listen_at(&own, budget::Service::Console, listeners, (&hosts, &[]), &handler).await?;
     Box::pin(keep_watch(host, running, &own, console, page_servers)).await;
     Ok(())
 }
