@@ -256,3 +256,64 @@ fn no_collation_or_weight_is_guessed() {
     assert_eq!(Collation::find("utf8mb4_turkish_ci"), None);
     assert_eq!(Collation::find("iso14651").unwrap().key("e\u{301}"), None);
 }
+
+fn random_value(ty: &Type, random: &Env) -> Value {
+    let bits = random.random();
+    let number = bits.cast_signed() >> (random.random() % 64);
+    match ty {
+        _ if bits.is_multiple_of(11) => Value::Null,
+        Type::Int8 => Value::Bigint(number),
+        Type::Float8 if bits.is_multiple_of(97) => Value::Double(f64::INFINITY),
+        Type::Float8 if bits.is_multiple_of(5) => Value::Double(f64::from_bits(bits)),
+        Type::Float8 => Value::Double((number >> 20) as f64 / 100.0),
+        _ => {
+            let factor = if bits.is_multiple_of(13) { 1 << 40 } else { 1 };
+            let scale = (random.random() % 21) as i32;
+            Value::decimal(Decimal::new(i128::from(number) * factor, scale))
+        }
+    }
+}
+
+#[test]
+fn a_running_aggregate_has_the_results_of_the_stored_state() {
+    for seed in 0..300 {
+        let random = Env::new(0, seed);
+        let ty = [Type::Int8, Type::Float8, Type::NUMERIC][seed as usize % 3].clone();
+        let name = ["sum", "avg", "count", "variance"][seed as usize / 3 % 4];
+        let (function, _) = aggregate(name, vec![Scalar::column(0, ty.clone())]).unwrap();
+        let (mut running, mut state) = (Running::default(), Value::Null);
+        let mut rows: Vec<(Value, i64)> = Vec::new();
+        for step in 0..30 {
+            let (value, weight) = match rows.pop_if(|_| random.random().is_multiple_of(4)) {
+                Some((value, weight)) => (value, -weight),
+                None => {
+                    let weight = [1, 1, 3, 1 << 35][random.random() as usize % 4];
+                    rows.push((random_value(&ty, &random), weight));
+                    rows[rows.len() - 1].clone()
+                }
+            };
+            function.accumulate(&mut running, std::slice::from_ref(&value), weight);
+            function.add(&mut state, &[value], weight);
+            if step % 10 == 9 {
+                let result = function.finish(running.state());
+                assert_eq!(result, function.finish(&state), "seed {seed}");
+            }
+        }
+    }
+}
+
+#[test]
+fn short_numbers_are_read_and_sorted_like_long_ones() {
+    for text in ["0", "-0.00", "7.", "-12.50", "007", "999999999999999999", "0.0000000000000001"] {
+        let short = read(text, &Type::NUMERIC);
+        assert_eq!(short.numeric(), &text.parse::<Decimal>().unwrap());
+        let long = Value::decimal(short.numeric().with_scale(40).unwrap());
+        let [mut short_key, mut long_key] = [Vec::new(), Vec::new()];
+        sort_key(&short, &Type::NUMERIC, false, false, &mut short_key);
+        sort_key(&long, &Type::NUMERIC, false, false, &mut long_key);
+        assert_eq!(short_key, long_key, "{text}");
+    }
+    for text in ["", "-", ".", "-.", "1.2.3", "1-"] {
+        from_text(text, &Type::NUMERIC, &Env::default()).unwrap_err();
+    }
+}

@@ -210,25 +210,3 @@ fn write_digits(digits: &[u8], scale: i32, is_negative: bool, out: &mut Vec<u8>)
         order::invert(&mut out[start..]);
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn short_numbers_are_read_and_sorted_like_long_ones() {
-        for text in
-            ["0", "-0.00", "7.", "-12.50", "007", "999999999999999999", "0.0000000000000001"]
-        {
-            let number = parse_small(text).unwrap();
-            assert_eq!(Ok(&number), text.parse::<Decimal>().as_ref());
-            let [mut short, mut long] = [Vec::new(), Vec::new()];
-            sort_key(&number, &mut short);
-            sort_key(&number.rounded(40, Rounding::Down), &mut long);
-            assert_eq!(short, long, "{text}");
-        }
-        for text in ["", "-", ".", "-.", "1.2.3", "1e3", " 1", "+1", "9223372036854775808"] {
-            assert_eq!(parse_small(text), None, "{text}");
-        }
-    }
-}
