@@ -343,6 +343,7 @@ class SecureNode:
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "super.users": "User:node;User:ANONYMOUS",
             "connect.listeners": self.connect_url,
+            "schema.registry.listeners": f"http://{LOOPBACK}:{nodes.free_port()}",
             "ksql.listeners": f"http://{LOOPBACK}:{nodes.free_port()}",
             "sql.postgres.listener": f"{LOOPBACK}:{self.sql_port}",
         }
@@ -374,7 +375,8 @@ def test_a_database_has_only_what_its_user_may_read(stack: ExitStack, directory:
         node.run("acme/admin", "user", "create", user, "--prefix", prefix, "--save", node.file(f"acme/{user}"))
     source = f"postgres://postgres@{LOOPBACK}:{postgres.port}/postgres"
     postgres.sql("postgres", "CREATE DATABASE target")
-    succeed(lambda: node.run("acme/admin", "copy", "create", NAME, source, source.removesuffix("postgres") + "target"))
+    ends = (source, source.removesuffix("postgres") + "target")
+    succeed(lambda: node.run("acme/admin", "copy", "create", NAME, *ends, "--event-format", "avro"))
 
     tables = "SELECT tablename FROM pg_tables WHERE schemaname IN ('public', 'sales') AND tablename !~ 'log' ORDER BY 1"
     for user, names in (("acme/admin", ["empty", "film", "orders"]), ("acme/ann", ["film"]), ("acme/bob", []),
