@@ -247,7 +247,7 @@ impl Running {
             tokio::select! {
                 biased;
                 _ = desired.changed() => backoff = REPLACED_BACKOFF.min(server.config.backoff_initial),
-                () = self.run_and_back_off(server, (&query, &origin), mode, &mut backoff) => {}
+                () = self.run_unless_held(server, (&query, &origin), mode, &mut backoff) => {}
             }
         }
     }
@@ -266,23 +266,48 @@ impl Running {
         tracing::info!("query {} was terminated", self.id);
     }
 
-    async fn run_and_back_off(
+    /// Runs it once, metered. If it is held, or the memory guard stops it, this waits until it is resumed.
+    async fn run_unless_held(
         &self,
         server: &Arc<Server>,
         query: (&Arc<PersistentQuery>, &Origin),
         mode: RunMode,
         backoff: &mut Duration,
     ) {
+        let pool = server.env.memory_pool();
+        let job = server.job_id(&self.id);
+        let cause = match pool.start_job(&job) {
+            Err(hold) => hold,
+            Ok(account) => {
+                let is_muted = mode == RunMode::Muted;
+                let run = Run { cuts: Arc::default(), rules: Arc::default(), account, is_muted };
+                let running = Box::pin(self.run_and_back_off(server, query, &run, backoff));
+                tokio::select! {
+                    biased;
+                    cause = run.account.stopped() => cause,
+                    () = server.env.metered(&run.account, running) => return,
+                }
+            }
+        };
+        let last = self.status.lock().application.clone();
+        if let Some(last) = last {
+            self.close(&last, false).await;
+        }
+        self.fail(server, pool.hold_of(&job).unwrap_or(cause).to_string());
+        pool.resumed(&job).await;
+        self.restarts.add(1);
+    }
+
+    async fn run_and_back_off(
+        &self,
+        server: &Arc<Server>,
+        query: (&Arc<PersistentQuery>, &Origin),
+        run: &Run,
+        backoff: &mut Duration,
+    ) {
         let began = server.env.now();
         let mut tasks = None;
-        let result = Box::pin(self.run_metered(server, query, mode, &mut tasks)).await;
-        let job = server.job_id(&self.id);
-        if let Some(hold) = server.env.memory_pool().hold_of(&job) {
-            self.fail(server, hold.to_string());
-            server.env.memory_pool().resumed(&job).await;
-            self.restarts.add(1);
-            return;
-        }
+        let result = self.run(server, query, run, &mut tasks).await;
         if result == Ok(End::Moved) {
             tracing::info!("query {} has moved to other servers", self.id);
             return;
@@ -329,31 +354,6 @@ impl Running {
             }
         }
         self.progress.send_replace(Progress::Settled);
-    }
-
-    /// As [`Self::run`], unless the query is held, and until the memory guard stops it.
-    async fn run_metered(
-        &self,
-        server: &Arc<Server>,
-        query: (&Arc<PersistentQuery>, &Origin),
-        mode: RunMode,
-        tasks: &mut Option<i32>,
-    ) -> Result<End, String> {
-        let started = server.env.memory_pool().start_job(&server.job_id(&self.id));
-        let account = started.map_err(|hold| hold.to_string())?;
-        let is_muted = mode == RunMode::Muted;
-        let run = Run { cuts: Arc::default(), rules: Arc::default(), account, is_muted };
-        let running = Box::pin(self.run(server, query, &run, tasks));
-        let cause = tokio::select! {
-            biased;
-            cause = run.account.stopped() => cause,
-            result = server.env.metered(&run.account, running) => return result,
-        };
-        let last = self.status.lock().application.clone();
-        if let Some(last) = last {
-            self.close(&last, false).await;
-        }
-        Err(cause.to_string())
     }
 
     /// Runs the application until it fails or moves. `tasks` gets the result of

@@ -75,13 +75,15 @@ fn a_dropped_column_of_a_change_event_fails_the_query_and_an_added_one_does_not(
     }
 }
 
-/// Returns the count of a query whose server is paused after the query has fixed its bounds, while
-/// all rows are written again and compacted.
-async fn count_while_compacted(
-    world: &World,
-    api: &Api,
-    session: &Session,
-) -> Result<i64, ApiError> {
+/// The smaller input of [`count_while_compacted`], and so the first. Its rows fill the query's buffer.
+async fn create_filler(world: &World) {
+    world.create("filler", 1, &[]).await;
+    world.append("filler", &[["1".to_owned(), json!({"n": 20_000}).to_string()]]).await;
+}
+
+/// Returns the count of a query that has fixed its bounds, and waits for its client while all rows are
+/// written again and compacted.
+async fn count_while_compacted(world: &World, session: &Session) -> Result<i64, ApiError> {
     let changes = [("segment.ms", "1000"), ("min.cleanable.dirty.ratio", "0")];
     let changes = changes.map(|(name, value)| (name.into(), ConfigChange::Set(value.into())));
     let admin = Admin::new(&world.cluster);
@@ -90,24 +92,28 @@ async fn count_while_compacted(
     let all = Vec::from_iter((1..=5).map(row));
     world.append("t", &all).await;
     // No store has the headers for a scan.
-    let query = "VALUES ((SELECT count(coalesce(_headers::text, ''))::int FROM t));";
+    let query = "SELECT 0 FROM filler, generate_series(1, filler.n::int) \
+                 UNION ALL SELECT count(coalesce(_headers::text, ''))::int FROM t;";
     let mut rows = Box::pin(session.query(query)).await.unwrap();
-    api.node.pause();
     for _ in 0..2 {
         world.sleep(2).await;
         world.append("t", &all).await;
     }
     world.sleep(20).await;
-    api.node.resume();
-    Ok(Box::pin(rows.next()).await?.unwrap()[0].values[0].int())
+    let mut count = 0;
+    while let Some(batch) = Box::pin(rows.next()).await? {
+        count += batch.iter().map(|row| row.values[0].int()).sum::<i64>();
+    }
+    Ok(count)
 }
 
 #[test]
 fn a_scan_reads_on_if_compaction_has_displaced_its_rows() {
     simulate(async |world| {
-        let (api, session) = world.launch("a", &[], |_| ());
+        let (_, session) = world.launch("a", &[], |_| ());
+        create_filler(world).await;
         world.create("t", 1, &[("cleanup.policy", "compact")]).await;
-        assert_eq!(count_while_compacted(world, &api, &session).await.unwrap(), 5);
+        assert_eq!(count_while_compacted(world, &session).await.unwrap(), 5);
         assert_eq!(session.notices.take_warnings(), [""; 0]);
     });
 }
@@ -116,15 +122,16 @@ fn a_scan_reads_on_if_compaction_has_displaced_its_rows() {
 fn a_scan_whose_bound_cannot_move_is_ahead_of_compaction_or_fails() {
     simulate(async |world| {
         let (api, session) = world.launch("a", &[], |_| ());
+        create_filler(world).await;
         api.execute(
             "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (partitions = 2, format = 'json');",
         )
         .await;
-        assert_eq!(count_while_compacted(world, &api, &session).await.unwrap(), 5);
+        assert_eq!(count_while_compacted(world, &session).await.unwrap(), 5);
         let no_lag = vec![("min.compaction.lag.ms".into(), ConfigChange::Set("0".into()))];
         let topic = Str::from_static("t");
         Admin::new(&world.cluster).alter_configs(TOPIC_RESOURCE, &topic, no_lag).await.unwrap();
-        let error = count_while_compacted(world, &api, &session).await.unwrap_err();
+        let error = count_while_compacted(world, &session).await.unwrap_err();
         assert_eq!(error.sql.unwrap().code, "40001");
     });
 }

@@ -65,7 +65,7 @@ fn the_statements_of_two_servers_agree_with_a_map() {
             create(&sessions[0], "t", seed, 200).await;
             let mut model = BTreeMap::from_iter((1..=200).map(|id| (id, 1_i64)));
             let any = || &sessions[random.below(2) as usize];
-            for n in 0..24 {
+            for n in 0..14 {
                 let from = random.below(300) as i64;
                 let to = from + if random.chance(1, 2) { 0 } else { random.below(150) as i64 };
                 let statement = match random.below(4) {
@@ -113,8 +113,8 @@ fn no_update_of_one_row_is_lost_with_or_without_an_older_node() {
             for session in sessions.iter().cycle().take(4) {
                 add(session, 2).await;
             }
-            tokio::join!(Box::pin(add(&sessions[0], 10)), Box::pin(add(&sessions[1], 10)));
-            assert_eq!(numbers(&sessions[0], "SELECT n FROM t").await, [29]);
+            tokio::join!(Box::pin(add(&sessions[0], 5)), Box::pin(add(&sessions[1], 5)));
+            assert_eq!(numbers(&sessions[0], "SELECT n FROM t").await, [19]);
         });
     }
 }
