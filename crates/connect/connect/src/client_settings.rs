@@ -256,7 +256,8 @@ mod tests {
             settings.cluster("c").map(|config| format!("{:?}", config.security))
         };
         let shown = security(&line("orders")).expect("a login");
-        assert!(shown.contains("orders") && !shown.contains("node"), "{shown}");
+        assert!(shown.contains("orders") && !shown.contains("\"node\""), "{shown}");
+        assert!(shown.contains("is_of_node: false"), "{shown}");
         let error = security("nonsense").expect_err("no login").to_string();
         assert!(error.contains("sasl.jaas.config"), "{error}");
     }
