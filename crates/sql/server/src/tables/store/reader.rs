@@ -150,11 +150,11 @@ impl Reader {
                     return Ok(keyed(&key, Content::Row(row)));
                 }
                 Err(error @ Error::Unavailable(_)) => return Err(error),
-                Err(_) if lacks_values() => {
-                    if let Unreadable::Partial { key, row } = decoder.identify(view)?
-                        && labels.unknown(&row).is_none()
-                    {
-                        return Ok(keyed(&key, Content::Partial(Some(row))));
+                // Only the decoder recognizes the placeholder in an array of integers.
+                Err(_) if self.shape.is_captured() => {
+                    if let Unreadable::Partial { key, row } = decoder.identify(view)? {
+                        let is_known = labels.unknown(&row).is_none();
+                        return Ok(keyed(&key, Content::Partial(is_known.then_some(row))));
                     }
                 }
                 Ok(Some(_)) | Err(_) => {}
