@@ -63,11 +63,14 @@ async fn query(session: &Session, sql: &str) -> Result<Vec<Vec<Value>>> {
     Ok(all)
 }
 
-/// The values of a result whose columns are all `bigint`.
+/// The values of a result whose columns all have integers.
 pub(super) async fn numbers(session: &Session, sql: &str) -> Vec<i64> {
     let rows = Box::pin(query(session, sql)).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
-    let number =
-        |value| if let Value::Bigint(it) = value { it } else { panic!("{sql}: {value:?}") };
+    let number = |value: Value| match value {
+        Value::Bigint(number) => number,
+        Value::Decimal(number) => number.to_string().parse().unwrap(),
+        other => panic!("{sql}: {other:?}"),
+    };
     rows.into_iter().flatten().map(number).collect()
 }
 
@@ -171,26 +174,25 @@ fn the_cost_follows_the_result_and_a_long_scan_is_complete_on_several_threads() 
     simulate(async |world| {
         let (api, session) = world.launch("a", &[("ksql.query.threads", "4")], |_| ());
         let start = start_ms(world);
-        Box::pin(fill(world, "small", 1_000)).await;
         Box::pin(fill(world, "large", 10_000)).await;
-        for sql in [
-            "SELECT count(*) FROM {}".to_owned(),
-            "SELECT n FROM {} ORDER BY _timestamp DESC LIMIT 10".to_owned(),
-            "SELECT n FROM {} WHERE _partition = 1 AND _offset BETWEEN 100 AND 110".to_owned(),
-            format!(
-                "SELECT sum(n)::bigint FROM {{}} WHERE {}",
-                between(start + 40_000, start + 45_000)
+        let range = between(start + 40_000, start + 45_000);
+        // The topic has 5 MB. A result costs at most two spans of each partition, or one first fetch.
+        for (sql, bytes_max) in [
+            ("SELECT count(*) FROM large".to_owned(), 10_000),
+            ("SELECT n FROM large ORDER BY _timestamp DESC LIMIT 10".to_owned(), 750_000),
+            (format!("SELECT sum(n) FROM large WHERE {range}"), 750_000),
+            (
+                "SELECT n FROM large WHERE _partition = 1 AND _offset BETWEEN 100 AND 110"
+                    .to_owned(),
+                300_000,
             ),
         ] {
-            let (_, small) =
-                traffic(world, &world.broker_node, &session, &sql.replace("{}", "small")).await;
-            let (_, large) =
-                traffic(world, &world.broker_node, &session, &sql.replace("{}", "large")).await;
-            assert!(large <= 2 * small, "{sql}: {small} and {large} bytes");
+            let (_, bytes) = traffic(world, &world.broker_node, &session, &sql).await;
+            assert!(bytes <= bytes_max, "{sql}: {bytes} bytes");
         }
-        let (requests, _) =
-            traffic(world, &api.node, &session, "SELECT max(n) FROM small WHERE _offset < 9").await;
-        assert!(requests <= 8, "{requests} requests");
+        let few = "SELECT max(n) FROM large WHERE _partition = 0 AND _offset < 9";
+        let (requests, _) = traffic(world, &api.node, &session, few).await;
+        assert!(requests <= 10, "{requests} requests");
         assert_eq!(traffic(world, &api.node, &session, "SELECT 1::bigint").await.0, 0);
         let all = "SELECT count(DISTINCT n), sum(n)::bigint FROM large";
         assert_eq!(numbers(&session, all).await, [10_000, 49_995_000]);
