@@ -61,7 +61,10 @@ fn a_channel_that_is_not_read_delays_no_other_and_loses_nothing() {
         let (mut near, mut stalled) = sides.channel().await;
         let bulk: Vec<u8> = (0..=250).collect::<Vec<u8>>().repeat(3 * WINDOW_BYTES / 251);
         let sent = bulk.clone();
-        let writing = env.spawn("bulk", async move { near.1.write_all(&sent).await.unwrap() });
+        let writing = env.spawn("bulk", async move {
+            near.1.write_all(&sent).await.unwrap();
+            drop(near);
+        });
         env.sleep(Duration::from_secs(1)).await;
         assert!(!writing.is_finished());
 
