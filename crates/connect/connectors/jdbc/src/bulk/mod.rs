@@ -26,6 +26,8 @@ use crate::postgres::{classify, execute};
 const SQL: Dialect = Dialect::Postgres;
 /// Fewer rows do not pay for the additional round trips.
 const ROWS_MIN: usize = 400;
+/// Wide rows pay sooner, and a batch has fewer of them.
+const CELLS_MIN: usize = 4_000;
 const UNDO: &str = "ROLLBACK TO bulk; RELEASE bulk";
 
 /// What a task knows of its target. It outlasts a connection, since a refusal costs the connection.
@@ -54,7 +56,8 @@ pub(crate) async fn insert(
     rows: &Rows<'_>,
     support: &mut Support,
 ) -> Result<bool, RemoteError> {
-    if rows.cells.len() < ROWS_MIN || support.refuses_copy {
+    let count = rows.cells.len();
+    if (count < ROWS_MIN && count * rows.columns.len() < CELLS_MIN) || support.refuses_copy {
         return Ok(false);
     }
     let table = SQL.table(rows.table);
