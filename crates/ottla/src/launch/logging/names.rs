@@ -58,6 +58,7 @@ pub(super) const CRATES: &[&str] = &[
     "ottla",
     "ottla_client",
     "ottla_streams",
+    "pipe",
     "peers",
     "push",
     "queue_admin",
