@@ -3,7 +3,8 @@
 
 use std::num::NonZeroUsize;
 
-use super::steps::{Phase, Step, Tier, short, xtask};
+use super::long_tests::Selection;
+use super::steps::{Phase, Step, Tier, short, workspace_tests, xtask};
 
 /// Most suites wait more than they compute, so two cores serve three of them.
 pub(super) const JOBS: NonZeroUsize = NonZeroUsize::new(3).unwrap();
@@ -28,6 +29,7 @@ const fn events(name: &'static str, minutes: u64, events: &'static str) -> Step 
 #[rustfmt::skip]
 pub(super) const GATE: &[Step] = &[
     xtask(Tier::Gate, "gate-programs", "interop --build-for-gate").during(Phase::Build).needs("python3 git").takes(45),
+    workspace_tests(Tier::Gate, "gate-long-tests", Selection::Long).takes(12),
     events("gate-platform-faults", 12, "kill,hang,network_partition,lost_disk,backlog,growth"),
     events("gate-platform-changes", 11, "topic_recreated,user_recreated,user_recreated_in_console,tenant_recreated,key_rotated,registry_away,store_away"),
     events("gate-platform-standby", 9, "failback,failover,failover_under_load"),

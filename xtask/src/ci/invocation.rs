@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::Path;
 use std::process::Command;
 
+use super::long_tests::Selection;
 use super::steps::{Action, RELEASE_BUILD, Step, Tier};
 use crate::{interop, workspace};
 
@@ -17,6 +18,8 @@ impl<'a> Invocation<'a> {
     /// Round 0 has the step's usual seeds, and each later round as many new ones.
     pub(super) fn new(step: &'a Step, round: u64) -> Self {
         let mut arguments = Vec::from_iter(step.action.arguments().into_iter().map(str::to_owned));
+        arguments
+            .extend(step.selection.into_iter().flat_map(Selection::arguments).map(str::to_owned));
         let mut variables =
             Vec::from_iter(step.variable.map(|(name, value)| (name.into(), value.into())));
         let mut set_default = |name: &str, value: &str| {

@@ -8,6 +8,7 @@ pub(crate) mod changed_tests;
 mod gate;
 mod history;
 mod invocation;
+mod long_tests;
 mod options;
 mod process;
 mod requirements;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::gate::GATE;
+use super::long_tests::Selection;
 use super::requirements;
 
 /// Up to `Full`, each tier includes the steps of those before it.
@@ -90,6 +91,8 @@ pub(super) struct Step {
     /// The commands that it needs, separated by spaces.
     pub(super) commands: &'static str,
     pub(super) seeds: Option<Seeds>,
+    /// For a step that runs the workspace's tests.
+    pub(super) selection: Option<Selection>,
     /// The products that it covers in the release gate, separated by spaces.
     pub(super) products: &'static str,
 }
@@ -161,12 +164,18 @@ const fn step(tier: Tier, name: &'static str, action: Action) -> Step {
         variable: None,
         commands: "",
         seeds: None,
+        selection: None,
         products: "",
     }
 }
 
 const fn cargo(tier: Tier, name: &'static str, arguments: &'static str) -> Step {
     step(tier, name, Action::Cargo(arguments))
+}
+
+pub(super) const fn workspace_tests(tier: Tier, name: &'static str, selection: Selection) -> Step {
+    let all = cargo(tier, name, "test --workspace --no-fail-fast").during(Phase::Test);
+    Step { selection: Some(selection), ..all }
 }
 
 pub(super) const fn xtask(tier: Tier, name: &'static str, arguments: &'static str) -> Step {
@@ -216,7 +225,7 @@ pub(super) const STEPS: &[Step] = &[
     // select the same targets, since `.ci/run` lints during the second and skips the first.
     cargo(Tier::Quick, "clippy", "clippy --quiet --workspace --all-targets --features ottla-operator/kubernetes -- -D warnings").during(Phase::Build).takes(12),
     cargo(Tier::Default, "build", "build --quiet --keep-going --workspace --all-targets --features ottla-operator/kubernetes").during(Phase::Build).takes(15),
-    cargo(Tier::Quick, "tests", "test --workspace --no-fail-fast").during(Phase::Test).takes(10),
+    workspace_tests(Tier::Quick, "tests", Selection::Short).takes(10),
     cargo(Tier::Default, "operator-tests", "test --package ottla-workspace-features --package ottla-operator --features ottla-operator/kubernetes").during(Phase::Test),
     xtask(Tier::Quick, "reference", "docs --check").during(Phase::Test),
     // Products meet real peers. The browser, Kubernetes and containers are left to the release gate.
