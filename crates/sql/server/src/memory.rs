@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use budget::{Account, Reservation};
+use budget::{Account, Reservation, SETTING, Size};
 use client_core::BoxFuture;
 use env::Env;
 
@@ -36,8 +36,8 @@ impl Session {
         let env = &self.server.env;
         let patience = async {
             env.sleep(NOTICE_DELAY).await;
-            self.notices
-                .push(Severity::Notice, "waiting for memory that other work holds".to_owned());
+            let notice = format!("waiting for {} of the memory pool ({SETTING})", Size(bytes));
+            self.notices.push(Severity::Notice, notice);
             env.sleep(self.wait_max.unwrap_or(WAIT_MAX)).await;
         };
         tokio::select! {
