@@ -44,6 +44,10 @@ impl Schedule {
         [self.commit, self.early_commit, self.checkpoint, self.purge].into_iter().flatten().min()
     }
 
+    pub(super) fn awaits_commit(&self) -> bool {
+        self.commit.is_some()
+    }
+
     pub(super) fn is_committing(&self) -> bool {
         self.is_committing
     }

@@ -9,6 +9,7 @@ mod calls;
 mod commit;
 mod output;
 mod output_topics;
+mod overruns;
 mod start;
 mod tasks;
 
@@ -30,6 +31,7 @@ use crate::supervisor::{Session, fail};
 use crate::task::Clock;
 use crate::{State, StreamsError, UncaughtErrorResponse};
 use commit::Schedule;
+use overruns::Overruns;
 use tasks::Tasks;
 
 /// The longest sleep of an idle thread.
@@ -61,6 +63,9 @@ pub(crate) struct StreamThread {
     /// The first fault since the last progress.
     failing_since: Option<Instant>,
     backoff: Backoff,
+    /// When it began to process what it has not committed.
+    work_began: Option<Instant>,
+    overruns: Overruns,
 }
 
 impl StreamThread {
@@ -79,6 +84,8 @@ impl StreamThread {
             control: instance.lifecycle.subscribe(),
             layout_epoch: instance.lifecycle.control().layout_epoch,
             failing_since: None,
+            work_began: None,
+            overruns: Overruns::default(),
             backoff: Backoff::new(Duration::from_millis(50), Duration::from_secs(5)),
             instance,
             session,
@@ -130,7 +137,7 @@ impl StreamThread {
         self.follow_layout().await?;
         if self.output.is_none() {
             let opened = Box::pin(async {
-                let mut output = Output::open(&self.session, &self.member, self.index).await?;
+                let mut output = Output::open(&self.session, &self.member, self.index, self.overruns).await?;
                 output.add_failed_topics().await.map(|()| output)
             });
             let Some(output) = self.instance.unless_stopping(opened).await else { return Ok(()) };
@@ -143,6 +150,7 @@ impl StreamThread {
         }
         let has_more = match &mut self.output {
             Some(output) if !is_paused => {
+                self.work_began.get_or_insert_with(|| self.instance.env().now());
                 let has_more = self.tasks.process(output)?;
                 output.ready().await?;
                 has_more
@@ -150,6 +158,9 @@ impl StreamThread {
             _ => false,
         };
         self.keep_schedule().await?;
+        if !self.schedule.awaits_commit() {
+            self.work_began = None;
+        }
         self.fetch(has_more, is_paused).await
     }
 
@@ -244,6 +255,11 @@ impl StreamThread {
     async fn recover(&mut self, fault: Fault) -> Result<(), StreamsError> {
         let instance = Arc::clone(&self.instance);
         let env = instance.env();
+        if let Some(began) = self.work_began.take() {
+            let before = self.running_since.map(|since| began.saturating_duration_since(since));
+            let configured = instance.config.producer().transaction_timeout;
+            self.overruns.note(configured, before.unwrap_or_default(), env.now() - began);
+        }
         if self.running_since.is_some_and(|since| env.now() - since >= RECOVERED_AFTER) {
             self.failing_since = None;
             self.backoff.reset();
@@ -309,7 +325,7 @@ impl StreamThread {
         let farewell = async {
             if instance.is_transactional() && !is_clean {
                 // Readers need not wait for `transaction.timeout.ms`.
-                Output::open(&self.session, &self.member, self.index).await?;
+                Output::open(&self.session, &self.member, self.index, Overruns::default()).await?;
             }
             self.member.leave().await.map_err(Fault::from)
         };

@@ -10,6 +10,7 @@ use env::Instant;
 use streams_core::{BoxError, Collector, DeferredPartitioner, OutputRecord, Partitioning};
 
 use super::output_topics::{self, OutputTopic, Writer};
+use super::overruns::Overruns;
 use crate::StreamsError;
 use crate::config::is_legal_name;
 use crate::error::{Fault, kafka};
@@ -57,12 +58,14 @@ impl Output {
         session: &Session,
         member: &group::Member,
         thread: usize,
+        overruns: Overruns,
     ) -> Result<Self, Fault> {
         let instance = Arc::clone(&session.instance);
         let transactional_id = instance
             .is_transactional()
             .then(|| group::transactional_id(instance.id(), &session.process_id, thread));
-        let config = ProducerConfig { transactional_id, ..instance.config.producer() };
+        let mut config = ProducerConfig { transactional_id, ..instance.config.producer() };
+        config.transaction_timeout = overruns.timeout(config.transaction_timeout);
         let refresh_due = instance.env().now() + config.metadata_age_max;
         let producer = member.producer(&instance.cluster, config);
         if instance.is_transactional() {
