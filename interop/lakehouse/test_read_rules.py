@@ -139,6 +139,20 @@ def test_readers_mask_a_record_that_is_older_than_the_rule(directory: Path, stac
     assert "secret" in node.run("record", "read", "people", "--raw").stdout
 
 
+def test_a_new_rule_masks_the_rows_that_sql_has_stored(directory: Path, stack: ExitStack) -> None:
+    node = Node(stack, directory)
+    node.lake.create("people", {"iceberg.enable": "false", "cleanup.policy": "compact"})
+    node.lake.produce("people", [{"key": b"1", "value": register(node.lake, "people") + b"\x0csecret\x08Oslo"}])
+    sql = node.connect()
+    sql.execute("""CREATE TABLE people (id int PRIMARY KEY, ssn text, city text)
+        WITH (topic = 'people', format = 'avro', key_format = 'json')""")
+    queries = ["SELECT ssn, city FROM people", "SELECT ssn, city FROM people WHERE id = 1"]
+    assert [sql.execute(it.encode()).fetchall() for it in queries] == [[("secret", "Oslo")]] * 2
+    register(node.lake, "people", MASK)
+    for query in queries:
+        until(query, lambda query=query: sql.execute(query.encode()).fetchall() == [("***", "Oslo")], 60)
+
+
 def test_readers_stop_at_a_rule_that_cannot_run(directory: Path, stack: ExitStack) -> None:
     node = Node(stack, directory)
     node.lake.create("people", {"iceberg.enable": "false"})

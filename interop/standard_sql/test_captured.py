@@ -47,6 +47,22 @@ def test_a_view_of_an_empty_table_follows_migrations(sql: Connection, database: 
     eventually("a null and its warning", read, ([(4, 6)], True), 30)
 
 
+def test_stored_rows_keep_the_toasted_values_that_an_update_lacks(sql: Connection, database: Connection) -> None:
+    database.execute("""ALTER TABLE t ADD note text, ADD numbers int[],
+        ALTER note SET STORAGE EXTERNAL, ALTER numbers SET STORAGE EXTERNAL""")
+    database.execute("""INSERT INTO t VALUES (1, 'DE', 0, repeat('x', 5000), NULL),
+        (2, 'DE', 0, NULL, ARRAY(SELECT generate_series(1, 2000)))""")
+    database.execute("UPDATE t SET n = 1")
+    for condition in ("", "WHERE id = 2"):
+        query = f"SELECT id, n, length(note), cardinality(numbers) FROM {{}} {condition} ORDER BY id"
+
+        def read(query: str = query) -> object:
+            statement = query.format("shop.public.t")
+            return sqlstate(sql, statement) or sql.execute(statement.encode()).fetchall()
+
+        eventually(query, read, database.execute(query.format("t").encode()).fetchall(), 30)
+
+
 def test_the_compatibility_of_a_subject_stays(node: StandardNode, database: Connection) -> None:
     path = "/config/shop.public.t-value"
     httpx.put(node.urls["schema.registry"] + path, json={"compatibility": "FULL"}, trust_env=False).raise_for_status()

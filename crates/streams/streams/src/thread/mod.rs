@@ -137,7 +137,8 @@ impl StreamThread {
         self.follow_layout().await?;
         if self.output.is_none() {
             let opened = Box::pin(async {
-                let mut output = Output::open(&self.session, &self.member, self.index, self.overruns).await?;
+                let mut output =
+                    Output::open(&self.session, &self.member, self.index, self.overruns).await?;
                 output.add_failed_topics().await.map(|()| output)
             });
             let Some(output) = self.instance.unless_stopping(opened).await else { return Ok(()) };
