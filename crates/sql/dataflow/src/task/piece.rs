@@ -10,6 +10,7 @@ use super::Task;
 use crate::graph::SLICE_WORK;
 
 const PIECE_BYTES: usize = 8 << 20;
+const RETRY_PIECE_BYTES: usize = 1 << 20;
 const SMALL_PIECE_BYTES: usize = if cfg!(test) { 1 } else { 256 << 10 };
 const SMALL_SLICE_WORK: usize = if cfg!(test) { 3 } else { SLICE_WORK };
 /// Work that writes little must not make the transaction time out either.
@@ -26,11 +27,13 @@ pub(super) struct Piece {
     memory: Reservation,
     /// The part of the reservation that the pool has agreed to.
     granted_bytes: usize,
+    /// Whether the work was taken up from the store. A piece may have outlasted its transaction.
+    pub(super) is_retry: bool,
 }
 
 impl Piece {
     pub(super) fn new(account: &Account) -> Self {
-        Self { memory: account.reservation(), granted_bytes: 0 }
+        Self { memory: account.reservation(), granted_bytes: 0, is_retry: false }
     }
 
     fn is_small(&self) -> bool {
@@ -38,7 +41,11 @@ impl Piece {
     }
 
     pub(super) fn bytes_max(&self) -> usize {
-        if self.is_small() { SMALL_PIECE_BYTES } else { PIECE_BYTES }
+        match (self.is_small(), self.is_retry) {
+            (true, _) => SMALL_PIECE_BYTES,
+            (false, true) => RETRY_PIECE_BYTES,
+            (false, false) => PIECE_BYTES,
+        }
     }
 
     fn cover(&mut self, bytes: usize) -> Result<()> {

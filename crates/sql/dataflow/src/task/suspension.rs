@@ -92,6 +92,7 @@ impl Task {
         let is_suspended = self.is_suspended();
         let was_stored = std::mem::replace(&mut self.suspension.is_stored, is_suspended);
         if !is_suspended {
+            self.piece.is_retry = false;
             return if was_stored {
                 self.graph.state(host).delete(keys::SUSPENDED)
             } else {
@@ -123,6 +124,7 @@ impl Task {
             ending,
             is_time_advanced: is_time_advanced.bool(),
         };
+        self.piece.is_retry = true;
         self.graph.restore(work, host)
     }
 }

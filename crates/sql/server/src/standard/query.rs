@@ -162,10 +162,12 @@ impl Session {
 
     /// Waits for the memory with which a query can always go on. A look-up by key needs none.
     async fn memory_to_begin(&self, plan: &QueryPlan, account: &Account) -> Result<Reservation> {
+        // In a tiny pool, the whole minimum would not fit beside what idle holders keep.
+        let operators = Executor::MEMORY_MIN.min(self.server.env.memory_pool().limit() / 4);
         if plan.is_subscription {
-            self.reserve(account, Executor::MEMORY_MIN).await
+            self.reserve(account, operators).await
         } else if plan.inputs.iter().any(|it| it.keys.is_none()) {
-            self.reserve(account, Executor::MEMORY_MIN + SCAN_BYTES).await
+            self.reserve(account, operators + SCAN_BYTES).await
         } else {
             Ok(account.reservation())
         }

@@ -259,5 +259,9 @@ fn a_query_waits_for_memory_ends_when_it_is_stopped_and_gives_all_back() {
             drop(held);
         };
         assert_eq!(tokio::join!(Box::pin(numbers(&session, sum)), release).0, [4_498_500]);
+
+        // A tiny pool, of which idle work keeps a part.
+        pool.set_limit(pool.reserved() + (6 << 20));
+        assert_eq!(Box::pin(numbers(&session, sum)).await, [4_498_500]);
     });
 }

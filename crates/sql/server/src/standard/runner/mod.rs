@@ -97,7 +97,8 @@ impl Runner {
         mut memory: Reservation,
     ) -> Result<Self> {
         let mode = if plan.is_subscription { Mode::Changes } else { Mode::Once };
-        let scan_memory = memory.split_off(memory.bytes().saturating_sub(Executor::MEMORY_MIN));
+        let scan_bytes = if plan.is_subscription { 0 } else { memory.bytes().min(SCAN_BYTES) };
+        let scan_memory = memory.split_off(scan_bytes);
         let executor =
             Box::new(Executor::new(&plan.query, mode, plan.env.clone(), memory, plan.bytes_max)?);
         let schemas = query_schemas(&session.server, &session.user, Some(thread.clone()));
