@@ -109,10 +109,11 @@ def update_under_a_view(rig: Rig) -> Iterable[Ending]:
             print(f"{view}: {error}")
             return "refused" if CAUSE in str(error) else None
 
-    result = rig.wait(f"{view} is current, or has stopped with its cause", ending, JOB_SECONDS)
-    with rig.sql() as sql:
-        sql.execute(f"DROP MATERIALIZED VIEW {view}")
-    return [result]
+    try:
+        return [rig.wait(f"{view} is current, or has stopped with its cause", ending, JOB_SECONDS)]
+    finally:
+        with rig.sql() as sql:
+            sql.execute(f"DROP MATERIALIZED VIEW {view}")
 
 
 def copy_from(rig: Rig) -> Iterable[Ending]:
