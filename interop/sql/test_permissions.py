@@ -149,7 +149,6 @@ def shared_plan(ann: Api, bob: Api, acls: Acls) -> None:
 def shared_count(ann: Api, bob: Api, acls: Acls) -> None:
     """A count fetches no record, and its plan is kept. It still needs `Read`, and a revocation holds at once."""
     body = {"sql": "SELECT count(*) FROM orders", "dialect": "postgres"}
-    acls.change(True, "bob", AclOperation.DESCRIBE, "orders")
     for _ in range(3):
         assert ann.post("/query-stream", body).text.splitlines()[1:] == ["[1]"]
     assert refusal(lambda: bob.post("/query-stream", body)) == DENIED
@@ -157,7 +156,6 @@ def shared_count(ann: Api, bob: Api, acls: Acls) -> None:
     eventually(lambda: bob.http.post("/query-stream", json=body).status_code, 200)
     acls.change(False, "bob", AclOperation.READ, "orders")
     assert str(DENIED) in bob.http.post("/query-stream", json=body).text
-    acls.change(False, "bob", AclOperation.DESCRIBE, "orders")
 
 
 @pytest.mark.requires("openssl")
