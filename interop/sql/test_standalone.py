@@ -41,8 +41,10 @@ def server(directory: pathlib.Path, name: str, properties: str, variables: dict[
 def test_standalone(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     broker, api = start(stack, nodes.Apache(directory / "broker"), kill=False), Api(local_url())
     variables = {"KSQL_BOOTSTRAP_SERVERS": broker.bootstrap, "KSQL_KSQL_SERVICE_ID": "shop_"}
+    # With transactions, the producer epochs below would count the commits.
+    properties = f"listeners={api.url}\nksql.service.id=overridden\nksql.streams.processing.guarantee=at_least_once"
     for count in (1, 2):
-        with server(directory, "interactive", f"listeners={api.url}\nksql.service.id=overridden", variables):
+        with server(directory, "interactive", properties, variables):
             eventually(lambda: api.http.get("/info").json()["KsqlServerInfo"]["ksqlServiceId"], "shop_")
             if count == 1:
                 api.execute(f"{STREAM} CREATE TABLE counts AS SELECT word, COUNT(*) AS n FROM words GROUP BY word;")
