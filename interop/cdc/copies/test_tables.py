@@ -66,7 +66,7 @@ def test_a_row_that_the_source_cannot_publish_parks_its_table(rig: Rig):
         INSERT INTO prices VALUES (1, 1), (2, 2); INSERT INTO files VALUES (1, 'a'), (2, 'b')""")
     rig.create()
     rig.source("INSERT INTO prices VALUES (3, 'NaN')")
-    rig.source("UPDATE files SET content = convert_to(repeat('x', 13000000), 'UTF8') WHERE id = 2")
+    rig.source("UPDATE files SET content = convert_to(repeat('x', 17000000), 'UTF8') WHERE id = 2")
     other_goes_on(rig)
     expect_failed(rig, prices="NaN", files="max.request.size")
 
