@@ -18,7 +18,7 @@ mod guard;
 mod holds;
 mod pool;
 mod reservation;
-mod service;
+mod services;
 #[cfg(test)]
 mod tests;
 mod waiting;
@@ -29,7 +29,7 @@ pub use guard::Guard;
 pub use holds::{JobEvent, JobId, Recorder};
 pub use pool::{Pool, ServiceUsage};
 pub use reservation::Reservation;
-pub use service::Service;
+pub use services::Service;
 
 /// The setting that sizes the pool.
 pub const SETTING: &str = "services.memory.bytes";
