@@ -3,6 +3,7 @@
 # ruff: noqa: E402
 import argparse
 import contextlib
+import functools
 import json
 import os
 import resource
@@ -309,7 +310,7 @@ def verify(bench: Bench) -> None:
     for table, width, count in bench.tables():
         with bench.copy(name := f"checked{width}", bench.target(name).url, table) as create:
             create()
-            bench.cost(OURS, f"verify, {width} columns", count, lambda name=name: bench.ottla_copy("verify", name))
+            bench.cost(OURS, f"verify, {width} columns", count, functools.partial(bench.ottla_copy, "verify", name))
 
 
 CASES = {"first": first_copy, "changes": changes, "analytics": analytics, "jdbc": jdbc, "verify": verify}

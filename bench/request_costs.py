@@ -13,7 +13,7 @@ import resource
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -104,7 +104,7 @@ def rest(bench: Bench, count: int) -> Columns:
 
 
 def among_few_and_many(
-    bench: Bench, count: int, fill: Callable[[range], object], requests: dict[str, Callable[[int], object]]
+    bench: Bench, count: int, fill: Callable[[range], object], requests: Mapping[str, Callable[[int], object]]
 ) -> Columns:
     """`fill` adds the objects of some numbers in any way. The first request adds one, and the others change it."""
 

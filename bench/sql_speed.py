@@ -139,7 +139,8 @@ def growth(bench: Bench) -> None:
     def side(case: str, rows: int) -> Side:
         topic, first = bench.data.topic(rows), rows // 2
         if case == "count":
-            statement, right = f"SELECT count(*) FROM {topic}", [(rows,)]
+            statement = f"SELECT count(*) FROM {topic}"
+            right: list[tuple[int, ...]] = [(rows,)]
         elif case == "newest":
             statement = f"SELECT id FROM {topic} ORDER BY _timestamp DESC LIMIT 10"
             right = [(n,) for n in sorted(range(max(rows - 100, 0), rows), key=timestamp_ms, reverse=True)[:10]]

@@ -284,7 +284,8 @@ def backup(rig: Rig) -> Iterable[Ending]:
         with contextlib.closing(Consumer({"bootstrap.servers": rig.cluster.bootstrap, "group.id": copy,
                                           "enable.partition.eof": True})) as consumer:
             consumer.assign([TopicPartition(copy, partition, OFFSET_BEGINNING) for partition in range(50)])
-            records, ended = [], set()
+            records = []
+            ended: set[int] = set()
             while len(ended) < 50 and (message := consumer.poll(TIMEOUT_SECONDS)) is not None:
                 if message.error():
                     ended.add(message.partition())

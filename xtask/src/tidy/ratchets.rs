@@ -20,13 +20,13 @@ const RATCHETS: &[Ratchet] = &[
         what: "statements of the form `let (a, b) = (x, y)`",
         instead: "write one statement for each value",
         count: joined_bindings,
-        allowed: 3541,
+        allowed: 3504,
     },
     Ratchet {
         what: "tuple fields of a closure's parameter, such as `it.0`",
         instead: "name the fields in a pattern or a struct",
         count: numbered_fields,
-        allowed: 930,
+        allowed: 929,
     },
     Ratchet {
         what: "results with a `String` as error",

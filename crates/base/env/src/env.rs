@@ -539,4 +539,3 @@ impl Worker {
         self.executor.spawn(name, future)
     }
 }
-

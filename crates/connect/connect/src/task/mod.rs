@@ -285,14 +285,8 @@ async fn run(
             let mut consumer = Consumer::new(&cluster, group);
             subscribe(&mut consumer, &settings)?;
             let conversion = (pipeline, Arc::new(errors));
-            let run = SinkRun::new(
-                context,
-                commands,
-                conversion,
-                consumer,
-                cluster.separate(),
-                batch_size,
-            );
+            let cluster = cluster.separate();
+            let run = SinkRun::new(context, commands, conversion, consumer, cluster, batch_size);
             run.run(sink.as_ref(), settings).await
         }
     }

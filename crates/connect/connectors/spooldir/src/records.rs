@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use connector::Data;
+use connector::{Data, Refused};
 use env::File;
 
 use crate::config::{Config, Format};
@@ -22,8 +22,8 @@ pub(crate) trait Records: Send {
     fn next(&mut self) -> Result<Option<Data>, String>;
 
     /// Finds the faults that [`Records::next`] would, and returns false at the end.
-    fn check_next(&mut self) -> Result<bool, String> {
-        Ok(self.next()?.is_some())
+    fn check_next(&mut self) -> Result<bool, Refused> {
+        Ok(self.next().map_err(Refused)?.is_some())
     }
 }
 

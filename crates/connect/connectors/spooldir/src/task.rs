@@ -202,7 +202,7 @@ impl Task {
             let checked = if needs_values {
                 self.next_value(&mut *file).map(|value| value.is_some())
             } else {
-                file.check_next().map_err(Refused)
+                file.check_next()
             };
             let fault = match checked {
                 Ok(true) => continue,

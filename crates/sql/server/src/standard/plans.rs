@@ -170,7 +170,10 @@ impl Session {
         needs.extend(plan.facts.schemas.keys().copied().map(Need::SchemaId));
         for need in needs {
             // A new binding reports the error, if it needs the fact.
-            Box::pin(facts::fetch(self, need.clone(), facts)).await.ok()?;
+            if let Err(error) = Box::pin(facts::fetch(self, need.clone(), facts)).await {
+                tracing::debug!("a kept plan is not used: {error}");
+                return None;
+            }
             if !plan.has_same(&need, facts) {
                 return None;
             }

@@ -5,7 +5,7 @@ mod rows;
 
 use std::sync::Arc;
 
-use connector::{Data, Field, Kind, Schema, Value};
+use connector::{Data, Field, Kind, Refused, Schema, Value};
 
 use self::rows::{Row, Rows, Syntax};
 use crate::config::Config;
@@ -167,15 +167,19 @@ impl Csv {
 }
 
 impl Records for Csv {
-    fn check_next(&mut self) -> Result<bool, String> {
+    fn check_next(&mut self) -> Result<bool, Refused> {
         // Without a given schema all fields are text, so only the width of a row can be wrong.
         let syntax = self.rows.syntax;
         let splits_characters =
             ![syntax.separator, syntax.quote, syntax.escape.unwrap_or(0)].is_ascii();
         if self.config.schema.is_some() || self.columns.is_empty() || splits_characters {
-            return Ok(self.next()?.is_some());
+            return Ok(self.next().map_err(Refused)?.is_some());
         }
-        Ok(self.read()? && self.check_width().map(|()| true)?)
+        let has_row = self.read().map_err(Refused)?;
+        if has_row {
+            self.check_width().map_err(Refused)?;
+        }
+        Ok(has_row)
     }
 
     fn next(&mut self) -> Result<Option<Data>, String> {
