@@ -202,6 +202,7 @@ fn everything_in_the_table_is_told() {
                     "kafka_consumer_",
                     "_console_",
                     "ottla_http_",
+                    "ottla_job_",
                     "ottla_memory_",
                     "_sql_",
                     "_backup_",
