@@ -133,6 +133,7 @@ const NOT_AT_ONCE: &[&str] = &[
     "ottla cluster rotate",
     "ottla install-tools",
     "ottla job adopt",
+    "ottla job resume",
     "ottla man",
     "ottla mirror",
     "ottla record read orders --f",
