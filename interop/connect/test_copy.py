@@ -129,6 +129,7 @@ def test_copies(directory: Path, stack: ExitStack, binary: Path) -> None:
     url = f"http://{LOOPBACK}:{free_port()}"
     settings = {**dict.fromkeys(NO_HTTP, ""), "connect.listeners": url, "connect.offset.flush.interval.ms": "1000"}
     settings["ksql.listeners"] = sql_url = f"http://{LOOPBACK}:{free_port()}"
+    settings["schema.registry.listeners"] = f"http://{LOOPBACK}:{free_port()}"
     overrides = [f"--override={name}={value}" for name, value in settings.items()]
     node = start(stack, WithFlags(directory / "node", *overrides, "--secure"))
     tools = directory / "tools"
